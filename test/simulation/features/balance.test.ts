@@ -6,6 +6,7 @@ import { bucketIdStrCrc32 } from '../../../runtime/src/sharding/core/bucket-id.t
 import { BucketLoads } from '../../../runtime/src/sharding/costs/bucket-loads.ts';
 import { outputOf } from '../../support/clients/tonearm-command.ts';
 import { shareCluster } from '../../support/clusters/shared-cluster.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 import { wrap } from '../product/wrap.ts';
 import { meter } from './fixtures/meter.ts';
 import { awaitRest, call, groupOf, oneLargeKey, ownersOf, WHALE } from './steps/one-large-key.ts';
@@ -57,6 +58,27 @@ describeSimulated('one key with a third of the bytes in memory', () => {
     assert.match((await move('--bucket', '301', '--to', 'set-1')).problems, /no bucket 301/);
     assert.match((await move('--bucket', '1', '--to', 'set-9')).problems, /it has set-1, set-2/);
     assert.match((await move('--to', 'set-1')).problems, /--key or --bucket/);
+    outputOf(await rebalance('unpin'));
+    outputOf(await rebalance('resume'));
+  });
+
+  it('finishes a move whose source crashes, and pins the bucket', async () => {
+    const from = await ownerOf(WHALE_BUCKET);
+    const to = (from % 3) + 1;
+    const source = await cluster().leaderOf(from - 1);
+    outputOf(await rebalance('pause'));
+    const moving = rebalance('move', '--bucket', `${WHALE_BUCKET}`, '--to', `set-${to}`);
+    const isReceiving = async (): Promise<boolean> =>
+      (await (await cluster().leaderOf(to - 1)).status()).replicaSet?.buckets.counts.receiving ===
+      1;
+    await waitUntil('the copy has begun', isReceiving, 5000, 1);
+    await source.crash();
+    await sleep(3000);
+    source.start();
+    const answer = await moving;
+    assert.match(answer.problems, /no leader/);
+    assert.match(outputOf(answer), new RegExp(`is on set-${to}, and pinned`));
+    assert.equal((await groupOf(cluster())).replicaSets[to - 1]?.pinned, 1);
     outputOf(await rebalance('unpin'));
     outputOf(await rebalance('resume'));
   });

@@ -1,8 +1,8 @@
 /** `tonearm rebalance move`, which puts one bucket on a replica set and pins it there. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { adminRequest } from '@tonearm/runtime/internal/contract';
+import { adminRequest, type OperationOutput } from '@tonearm/runtime/internal/contract';
 import { CommandError } from '../../command-error.ts';
-import { callAdmin } from '../../connection/admin-client.ts';
+import { callAdmin, isRefusal } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
 import { printable } from '../../terminal/columns.ts';
@@ -21,7 +21,11 @@ interface Located {
   readonly bucket: number;
 }
 
+type Placing = OperationOutput<'moveBucket'>;
+
 const POLL_MS = 200;
+/** How long the command waits for a replica set to get a leader again. */
+const FAILOVER_MS = 60_000;
 const PROGRESS_MS = 5000;
 
 export async function moveBucket(options: MoveOptions, console: Console): Promise<void> {
@@ -30,7 +34,8 @@ export async function moveBucket(options: MoveOptions, console: Console): Promis
     ...(await locate(target, options)),
     to: options.to,
   });
-  let placing = await callAdmin(target, request);
+  const ask = (): Promise<Placing> => callAdmin(target, request);
+  let placing = await despiteFailover(ask, false);
   for (let toldMs = performance.now(); placing.state !== 'pinned';) {
     if (performance.now() - toldMs >= PROGRESS_MS) {
       toldMs = performance.now();
@@ -42,7 +47,7 @@ export async function moveBucket(options: MoveOptions, console: Console): Promis
       );
     }
     await sleep(POLL_MS);
-    placing = await callAdmin(target, request);
+    placing = await despiteFailover(ask, true);
   }
   const { group, bucket, to } = placing;
   const ofGroup = group === 'default' ? '' : ` --group ${group}`;
@@ -51,6 +56,28 @@ export async function moveBucket(options: MoveOptions, console: Console): Promis
       ? JSON.stringify({ group, bucket, to, isPinned: true }, undefined, 2)
       : `Bucket ${bucket} of group ${group} is on ${to}, and pinned there. To let it move again, run: tonearm rebalance unpin ${bucket}${ofGroup}`,
   );
+}
+
+/**
+ * A source that loses its leader forgets the move, after it may have unpinned the bucket. The repeated request starts the
+ * move again, or pins the bucket where it has arrived.
+ */
+async function despiteFailover(ask: () => Promise<Placing>, hasBegun: boolean): Promise<Placing> {
+  const endMs = performance.now() + FAILOVER_MS;
+  for (let tries = 0; ; tries++) {
+    try {
+      return await ask();
+    } catch (error) {
+      const isFailover = ['NO_LEADER', 'NOT_LEADER'].some((code) => isRefusal(error, code));
+      if (!isFailover || performance.now() > endMs) {
+        if (hasBegun || isFailover)
+          notify('The bucket may still move, and may have lost its pin. Run this command again.');
+        throw error;
+      }
+      if (tries === 0) notify('A replica set has no leader. Waiting for up to a minute.');
+      await sleep(5 * POLL_MS);
+    }
+  }
 }
 
 /** A key as it is typed can have several meanings, such as the number 7 and the string. Those with rows come first. */
@@ -62,6 +89,7 @@ async function locate(target: AdminTarget, options: MoveOptions): Promise<Locate
   const used = matches.filter((match) => match.spaces.some(({ rows }) => rows > 0));
   const meanings = used.length > 0 ? used : matches;
   const [first] = meanings;
+  if (used.length === 0) notify(printable(`The key ${key} has no rows.`));
   if (first === undefined) throw new CommandError(printable(`No space has keys like ${key}.`));
   if (meanings.every((one) => one.group === first.group && one.bucketId === first.bucketId))
     return { group: first.group, bucket: first.bucketId };

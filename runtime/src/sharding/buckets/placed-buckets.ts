@@ -37,7 +37,7 @@ export class PlacedBuckets {
   }
 
   async move({ id, to }: BucketRequest<'move'>): Promise<BucketResult<'move'>> {
-    const { clock } = this.#options;
+    const { clock, storage } = this.#options;
     const nowMs = clock.monotonicMs();
     if (nowMs - (this.#moves.get(id)?.failedMs ?? nowMs) > FAILURE_MS) this.#moves.delete(id);
     const move = this.#moves.get(id) ?? this.#start(id, to);
@@ -48,6 +48,7 @@ export class PlacedBuckets {
       return { bytes: move.sentBytes() };
     } catch (error) {
       this.#moves.delete(id);
+      if (!storage.isWritable) throw new ClusterError('NOT_LEADER');
       const why = error instanceof Error ? error.message.replace(/\.$/, '') : String(error);
       throw new ClusterError('STATE_FORBIDS', { message: `Bucket ${id} has not moved: ${why}.` });
     }

@@ -5,6 +5,7 @@
 import type { BucketPlacing, MoveRequest } from '../../contract/admin/rebalancer-overview.ts';
 import type { VshardGroup } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { PeerError } from '../../net/peers.ts';
 import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { LIMIT_NAMES, RESOURCES, whyNoIntake } from '../core/intake.ts';
 import { bucketMethods } from '../peer-methods.ts';
@@ -16,7 +17,17 @@ type Survey = Pick<BucketSurvey, 'askWithIntake' | 'askCosts' | 'call'>;
 
 const MIB = 1024 ** 2;
 
-export async function moveBucket(
+export async function moveBucket(...given: Parameters<typeof advance>): Promise<BucketPlacing> {
+  try {
+    return await advance(...given);
+  } catch (error) {
+    if (!(error instanceof PeerError)) throw error;
+    const message = `A leader did not respond: ${error.message}. See "tonearm failover status".`;
+    throw new ClusterError('NO_LEADER', { message, cause: error });
+  }
+}
+
+async function advance(
   survey: Survey,
   { bucket_count: bucketCount }: VshardGroup,
   { group, bucket, to: wanted }: MoveRequest,

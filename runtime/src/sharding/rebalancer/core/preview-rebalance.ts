@@ -4,6 +4,7 @@ import type { RebalancePreview } from '../../../contract/admin/rebalancer-overvi
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import type { Balance } from '../../../contract/vshard-options.ts';
 import { describePlan, loadsOf, type ObservedReplicaSet } from './decide-rebalance.ts';
+import { describeSkew } from './describe-skews.ts';
 import { findBlockers } from './find-blockers.ts';
 import { type Move, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
 
@@ -24,18 +25,24 @@ export function previewRebalance(
   if (plan.kind === 'unmeasured') return undefined;
   const moves = plan.kind === 'move' ? plan.moves : [];
   const sum = (of: readonly Move[]): number => of.reduce((all, { buckets }) => all + buckets, 0);
+  const nameOf = (uuid: string): string => observed.find((one) => one.uuid === uuid)?.name ?? uuid;
+  const skews = (plan.excess ?? []).map((one) => describeSkew(one, nameOf(one.uuid)).message);
+  const pins = loads
+    .filter(({ weight, pinned }) => moves.length > 0 && weight === 0 && pinned > 0)
+    .map(
+      ({ uuid }) => `${nameOf(uuid)} keeps its pinned buckets until tonearm rebalance unpin is run`,
+    );
   return {
-    reason: describePlan(plan, observed).reason,
-    blockers: findBlockers(observed, plan).map(({ reason }) => reason),
+    reason: skews.join(' ').replace(/\.$/, '') || describePlan(plan, observed).reason,
+    blockers: [...findBlockers(observed, plan).map(({ reason }) => reason), ...pins],
     moves: moves.map((move) => {
       const { from, to, buckets } = move;
       return { from, to, buckets, bytes: bytesOf(move, loads) };
     }),
     replicaSets: loads.map(({ uuid, weight, buckets }) => {
-      const name = observed.find((one) => one.uuid === uuid)?.name ?? uuid;
       const given = sum(moves.filter(({ from }) => from === uuid));
       const taken = sum(moves.filter(({ to }) => to === uuid));
-      return { uuid, name, weight, buckets, then: buckets - given + taken };
+      return { uuid, name: nameOf(uuid), weight, buckets, then: buckets - given + taken };
     }),
   };
 }

@@ -61,7 +61,8 @@ export function noteProgress(
   // not negative.
   const samples = left > before.left ? [] : recent;
   return {
-    moved: moved + Math.max(0, before.left - left),
+    // `left` also falls when orders are withdrawn. Counters that are seen for the first time may be from earlier moves.
+    moved: moved + (before.samples.length === 0 ? 0 : growthOf('moved')),
     bytes: bytes + growthOf('bytes'),
     left,
     samples: [...samples, { atMs: nowMs, left }],
