@@ -6,6 +6,7 @@ import { bucketsViewSchema, rebalancerViewSchema } from '../contract/sharding.ts
 import type { PeerMethods, PeerRequest, PeerResult } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';
 import { bucketCoverSchema } from '../storage/core/buckets/bucket-cover.ts';
+import { costReportSchema } from './core/cost-report.ts';
 import { intakeSchema } from './core/intake.ts';
 import {
   askSchema,
@@ -15,7 +16,6 @@ import {
   endSchema,
   outcomeSchema,
 } from './core/transfer-messages.ts';
-import { costReportSchema } from './costs/cost-report.ts';
 
 /** Whether a transfer's destination can take large chunks. */
 const LOAD = unchecked<{ readonly isIdle?: boolean }>();

@@ -27,12 +27,19 @@ function adminOf(world: MovingBuckets): AdminApi {
     });
   const survey: GroupKeeper['survey'] = {
     ask,
+    askCosts: async (observed) => observed,
     askWithIntake: ask,
     call: typedCalls((uuid, method, body) => world.passing(world.setOf(uuid).ask(method, body))),
   };
   const groups = { groups: () => ({ default: {} }) } as unknown as RebalancerApiOptions['groups'];
-  const rebalancer = (): GroupKeeper => ({ survey, chosenFor: () => undefined });
-  return { rebalancer: rebalancerApi({ rebalancer, groups }) } as AdminApi;
+  const rebalancer = (): GroupKeeper => ({
+    survey,
+    chosenFor: () => undefined,
+    balanceOf: () => 'size',
+  });
+  return {
+    rebalancer: rebalancerApi({ rebalancer, groups, clock: { sleep: async () => undefined } }),
+  } as AdminApi;
 }
 
 it('tonearm repair buckets saves the rows of a copy, and only then drops it', async (context) => {

@@ -69,11 +69,10 @@ async function despiteFailover(ask: () => Promise<Placing>, hasBegun: boolean): 
       return await ask();
     } catch (error) {
       const isFailover = ['NO_LEADER', 'NOT_LEADER'].some((code) => isRefusal(error, code));
-      if (!isFailover || performance.now() > endMs) {
-        if (hasBegun || isFailover)
-          notify('The bucket may still move, and may have lost its pin. Run this command again.');
-        throw error;
-      }
+      const givesUp = !isFailover || performance.now() > endMs;
+      if (givesUp && (hasBegun || isFailover))
+        notify('The bucket may still move, and may have lost its pin. Run this command again.');
+      if (givesUp) throw error;
       if (tries === 0) notify('A replica set has no leader. Waiting for up to a minute.');
       await sleep(5 * POLL_MS);
     }

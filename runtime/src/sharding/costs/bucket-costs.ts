@@ -14,8 +14,8 @@ import type {
   StoredBytes,
 } from '../../storage/core/memory/buckets/bucket-sizes.ts';
 import type { BucketTable } from '../../storage/core/memory/buckets/bucket-table.ts';
+import type { CostReport } from '../core/cost-report.ts';
 import { BucketLoads, LOAD_PERIOD_MS } from './bucket-loads.ts';
-import type { CostReport } from './cost-report.ts';
 
 export interface SizeSource {
   /** Returns the size of all sharded spaces of the application. */

@@ -14,8 +14,8 @@ import type {
   RebalancerView,
 } from '../../../contract/sharding.ts';
 import type { Balance } from '../../../contract/vshard-options.ts';
+import type { CostReport } from '../../core/cost-report.ts';
 import type { Intake } from '../../core/intake.ts';
-import type { CostReport } from '../../costs/cost-report.ts';
 import { describeSkew } from './describe-skews.ts';
 import { type Blocker, findBlockers } from './find-blockers.ts';
 import {

@@ -1,6 +1,7 @@
 /** Turns what a leader reports about its buckets and its room into the input of the planner. */
 import { MEMORY_SHARE_MAX } from '../../../contract/capacity/memory-use.ts';
 import type { BucketsView } from '../../../contract/sharding.ts';
+import type { CostReport } from '../../core/cost-report.ts';
 import {
   type Intake,
   isFilled,
@@ -8,7 +9,6 @@ import {
   type Resource,
   type Room,
 } from '../../core/intake.ts';
-import type { CostReport } from '../../costs/cost-report.ts';
 import type { BucketCost } from './placement/placement.ts';
 
 export interface RoomReport {
