@@ -5,21 +5,23 @@
 import type { OperatorStatus } from '@tonearm/runtime/internal/contract';
 
 /** The operator's status, which is undefined until the operator has reported it. */
-type Operator =
-  Pick<OperatorStatus, 'namespace' | 'cluster' | 'templates' | 'kubeconfig'> | undefined;
+type Operator = (Scope & Pick<OperatorStatus, 'templates'>) | undefined;
+
+/** Where a Cluster is. */
+export type Scope = Pick<OperatorStatus, 'namespace' | 'cluster' | 'kubeconfig'>;
 
 export function quote(word: string): string {
   return /^[\w./=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** Under `tonearm up`, the command names its kubeconfig, so that it cannot reach the cluster of the current context. */
-function scopeOf(operator: Operator): readonly string[] {
+function scopeOf(operator: Scope | undefined): readonly string[] {
   if (operator === undefined) return [];
   const { kubeconfig, namespace } = operator;
   return [...(kubeconfig === undefined ? [] : ['--kubeconfig', kubeconfig]), '-n', namespace];
 }
 
-function kubectl(operator: Operator, ...words: readonly string[]): string {
+export function kubectl(operator: Scope | undefined, ...words: readonly string[]): string {
   return ['kubectl', ...scopeOf(operator), ...words].map(quote).join(' ');
 }
 

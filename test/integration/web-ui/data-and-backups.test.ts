@@ -191,7 +191,7 @@ describe('the Data and Backups pages of the shop', { skip }, () => {
     await tab.fill('Time', '2020-01-01T00:00:00Z');
     await tab.sees(`Enter a time from ${time}`);
     await tab.fill('Time', time);
-    await tab.sees('kubectl apply', tab.dialog);
+    await tab.sees('apply -f shop-copy.yaml', tab.dialog);
     await tab.audit('restore');
     await tab.assertFitsPhone();
     const [write = '', apply, local] = await tab.dialog.locator('code').allInnerTexts();
@@ -199,7 +199,7 @@ describe('the Data and Backups pages of the shop', { skip }, () => {
       local ?? '',
       new RegExp(`tonearm up .*s3://${S3_BUCKET}.*--restore-time '?${time}`),
     );
-    const env = { ...process.env, KUBECONFIG: up.kubeconfig, HOME: up.folder };
+    const env = { ...process.env, KUBECONFIG: '/dev/null', HOME: up.folder };
     const script = `${write} && ${apply} --dry-run=server -o json`;
     const { stdout } = await promisify(execFile)('sh', ['-c', script], { cwd: up.folder, env });
     const { metadata, spec } = JSON.parse(stdout) as Cluster;

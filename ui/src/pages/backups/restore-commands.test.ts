@@ -43,4 +43,11 @@ describe('the commands for a restore', () => {
     const { write } = kubernetesRestore({ namespace: 'db', cluster: 'shop' }, encrypted);
     assert.match(write, /"from":"\/spec\/backup\/encryption".* > shop-copy.yaml$/);
   });
+
+  it('cannot reach the current context of kubectl from a local cluster', () => {
+    const local = { namespace: 'db', cluster: 'shop', kubeconfig: '/state/kubeconfig' };
+    const { write, create } = kubernetesRestore(local, encrypted);
+    for (const command of [write, create])
+      assert.match(command, /^kubectl --kubeconfig \/state\/kubeconfig -n db /);
+  });
 });

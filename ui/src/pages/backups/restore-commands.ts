@@ -1,6 +1,6 @@
 /** Builds the commands that restore a new cluster to a chosen time. */
 import type { BackupOverview } from '@tonearm/runtime/internal/contract';
-import { quote } from '../../kubectl.ts';
+import { kubectl, quote, type Scope } from '../../kubectl.ts';
 
 export type Range = BackupOverview['recoverable'][number];
 
@@ -60,9 +60,10 @@ export function localRestore(
  * original's destination, with the same Secrets, and has none of its own.
  */
 export function kubernetesRestore(
-  { namespace, cluster }: { readonly namespace: string; readonly cluster: string },
+  scope: Scope,
   { clusterUuid, time, isEncrypted }: Restore,
 ): { readonly write: string; readonly create: string } {
+  const { namespace, cluster } = scope;
   const name = `${cluster}-copy`;
   const restore = '/spec/bootstrap/restore';
   const bootstrap = { mode: 'Restore', restore: { cluster: clusterUuid, time } };
@@ -81,9 +82,12 @@ export function kubernetesRestore(
     { op: 'remove', path: '/status' },
   ];
   const words = [
-    ...['kubectl', '-n', namespace, 'patch', `tcl/${cluster}`, '--dry-run=client', '-o', 'yaml'],
+    ...['patch', `tcl/${cluster}`, '--dry-run=client', '-o', 'yaml'],
     ...['--type=json', '-p', JSON.stringify(patch)],
   ];
-  const file = quote(`${name}.yaml`);
-  return { write: `${words.map(quote).join(' ')} > ${file}`, create: `kubectl apply -f ${file}` };
+  const file = `${name}.yaml`;
+  return {
+    write: `${kubectl(scope, ...words)} > ${quote(file)}`,
+    create: kubectl(scope, 'apply', '-f', file),
+  };
 }
