@@ -151,7 +151,8 @@ describe('the Data and Backups pages of the shop', { skip }, () => {
       await call('checkout', { customer_id: 'jim', items: [{ sku, quantity: 1 }] });
     await tab.go('data?tab=keys&key=nobody');
     await tab.sees('The key nobody has no rows or jobs');
-    await tab.go('data?tab=keys&key=jim');
+    await tab.fill('Sharding key', ' jim ');
+    await tab.press('Look up');
     await tab.follow('order');
     await showsColumn('number', ['1', '2', '3']);
     assert.equal(await tab.field('Replica set').inputValue(), '');

@@ -33,7 +33,8 @@ export function KeyLookup(): ReactNode {
           className="card-body"
           onSubmit={(event) => {
             event.preventDefault();
-            const typed = formValues(event.currentTarget).text('key');
+            // A pasted key often has a stray space. A key that really has one can be written in quotes.
+            const typed = formValues(event.currentTarget).text('key').trim();
             if (typed === key) void query.refetch();
             else setParams({ key: typed });
           }}
