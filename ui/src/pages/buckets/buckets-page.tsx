@@ -9,31 +9,16 @@ import { type Overview, pollInterval, useGet, useRights } from '../../api/querie
 import { ActionButton } from '../../components/action-button.tsx';
 import { ask } from '../../components/ask.tsx';
 import { NumberField, Select } from '../../components/fields.tsx';
-import {
-  Badge,
-  Card,
-  Page,
-  Progress,
-  Tabs,
-  type Tone,
-  useChoice,
-} from '../../components/layout.tsx';
+import { Badge, Card, Page, Progress, Tabs, useChoice } from '../../components/layout.tsx';
 import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { bytes, count, duration } from '../../format.ts';
 import { href } from '../../shell/route.ts';
+import { judgeBalance } from './balance-state.ts';
 import { OwnerMap } from './bucket-map.tsx';
 import { Moves } from './moves.tsx';
 import { Weights } from './weights.tsx';
 
 type Settings = Overview['vshard_groups'][number];
-
-const STATES: Readonly<Record<RebalancerView['state'], readonly [Tone, string]>> = {
-  balanced: ['good', 'Balanced'],
-  moving: ['info', 'Rebalancing'],
-  waiting: ['warn', 'Waiting'],
-  paused: ['warn', 'Paused'],
-  off: ['neutral', 'Off'],
-};
 
 export function BucketsPage({ overview }: { overview: Overview }): ReactNode {
   const query = useGet<RebalancerOverview>('rebalancer', pollInterval(overview) / 2);
@@ -119,15 +104,9 @@ function Controls({ settings }: { settings: Settings }): ReactNode {
   );
 }
 
-function badgeOf({ state, byCosts }: RebalancerView): readonly [Tone, string] {
-  const isUneven = state === 'balanced' && byCosts !== undefined && byCosts.skews.length > 0;
-  return isUneven ? ['warn', 'Uneven'] : STATES[state];
-}
-
 function Ownership({ group }: { group: BalancedGroup }): ReactNode {
   const { view, rebalancer } = group;
-  const [tone, text] =
-    view === null ? (['neutral', rebalancer ? 'No response' : 'Off'] as const) : badgeOf(view);
+  const [tone, text] = judgeBalance(group);
   const state = (
     <span role="status">
       <Badge tone={tone}>{text}</Badge>

@@ -1,26 +1,12 @@
-import type {
-  MigrationState,
-  MigrationsOverview,
-  MigrationView,
-} from '@tonearm/runtime/internal/contract';
+import type { MigrationsOverview, MigrationView } from '@tonearm/runtime/internal/contract';
 import type { ReactNode } from 'react';
 import { POLL_MS, useGet } from '../../api/queries.ts';
-import { Badge, Card, Table, type Tone } from '../../components/layout.tsx';
+import { Badge, Card, Table } from '../../components/layout.tsx';
 import { Empty, Loaded, Notice } from '../../components/states.tsx';
 import { count, dateTime, sum } from '../../format.ts';
+import { judgeMigration } from './migration-state.ts';
 
 type Run = MigrationView & { readonly set: string };
-
-/**
- * The migration states in order of precedence. If replica sets differ, the page shows the first state in this list that
- * any of them is in.
- */
-const STATES: readonly (readonly [MigrationState, Tone])[] = [
-  ['failed', 'bad'],
-  ['running', 'info'],
-  ['pending', 'neutral'],
-  ['done', 'good'],
-];
 
 export function Migrations(): ReactNode {
   const query = useGet<MigrationsOverview>('migrations', 2 * POLL_MS);
@@ -59,6 +45,7 @@ export function Migrations(): ReactNode {
                       key={name}
                       name={name}
                       runs={runs.filter((run) => run.name === name)}
+                      silentSets={silent.length}
                     />
                   ))}
                 </Table>
@@ -71,9 +58,12 @@ export function Migrations(): ReactNode {
   );
 }
 
-function Migration({ name, runs }: { name: string; runs: readonly Run[] }): ReactNode {
-  const [state, tone = 'neutral'] =
-    STATES.find(([one]) => runs.some((run) => run.state === one)) ?? [];
+function Migration(props: { name: string; runs: readonly Run[]; silentSets: number }): ReactNode {
+  const { name, runs, silentSets } = props;
+  const [tone, state] = judgeMigration(
+    runs.map((run) => run.state),
+    silentSets > 0,
+  );
   return (
     <tr>
       <th scope="row">{name}</th>
@@ -81,7 +71,7 @@ function Migration({ name, runs }: { name: string; runs: readonly Run[] }): Reac
         <Badge tone={tone}>{state}</Badge>
       </td>
       <td className="number">
-        {runs.filter((run) => run.state === 'done').length} of {runs.length}
+        {runs.filter((run) => run.state === 'done').length} of {runs.length + silentSets}
       </td>
       <td className="number">{count(sum(runs.map(({ rows }) => rows)))}</td>
       <td>
