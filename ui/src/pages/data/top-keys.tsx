@@ -6,7 +6,7 @@ import { KeyLink } from '../../components/key-link.tsx';
 import { Card, Table } from '../../components/layout.tsx';
 import { MissingInstances } from '../../components/missing-instances.tsx';
 import { Empty, Loaded, Notice } from '../../components/states.tsx';
-import { bytes, count } from '../../format.ts';
+import { bytes, count, dateTime } from '../../format.ts';
 
 export function Busiest(): ReactNode {
   const query = useGet<BusiestKeys>('top/busiest', 5000);
@@ -25,7 +25,7 @@ export function Busiest(): ReactNode {
               >
                 {keys.map(({ key, calls, runMs, replicaSet, sources }) => (
                   <tr key={`${replicaSet} ${key}`}>
-                    <th scope="row">
+                    <th scope="row" className="wraps">
                       <KeyLink text={key} />
                     </th>
                     <td className="number">{count(calls)}</td>
@@ -33,7 +33,7 @@ export function Busiest(): ReactNode {
                       {runMs > 0 && `${((100 * runMs) / totalMs).toFixed(1)}%`}
                     </td>
                     <td>{replicaSet}</td>
-                    <td>{sources.join(', ')}</td>
+                    <td className="wraps">{sources.join(', ')}</td>
                   </tr>
                 ))}
               </Table>
@@ -47,10 +47,11 @@ export function Busiest(): ReactNode {
 
 export function Largest(): ReactNode {
   const query = useGet<LargestKeys>('top/largest', false, false);
+  const measured = query.data === undefined ? '' : ` Measured at ${dateTime(query.dataUpdatedAt)}.`;
   return (
     <Card
       title="Largest keys"
-      subtitle="To find them, each leader reads rows for up to five seconds."
+      subtitle={`To find them, each leader reads rows for up to five seconds.${measured}`}
       actions={
         <button
           type="button"
@@ -83,13 +84,13 @@ function drawLargest({ keys, partial, missing }: LargestKeys): ReactNode {
       <Table label="Largest keys" columns={['Key', '>Size', '>Rows', 'Replica set', 'Spaces']}>
         {keys.map((one, at) => (
           <tr key={at}>
-            <th scope="row">
+            <th scope="row" className="wraps">
               <KeyLink text={one.key} />
             </th>
             <td className="number">{bytes(one.bytes)}</td>
             <td className="number">{count(one.rows)}</td>
             <td>{one.replicaSet}</td>
-            <td>{one.spaces.join(', ')}</td>
+            <td className="wraps">{one.spaces.join(', ')}</td>
           </tr>
         ))}
       </Table>
