@@ -73,7 +73,7 @@ export function Weights({
     >
       <Card
         title="Storages"
-        subtitle={`Balanced by ${group.balance}. Type other weights to see what would move.`}
+        subtitle={`Balanced by ${measureOf(group)}. Type other weights to see what would move. Disk counts only disk spaces, and Load is the run time of calls.`}
         actions={button}
       >
         <Table
@@ -131,6 +131,11 @@ export function Weights({
       </Card>
     </form>
   );
+}
+
+function measureOf({ balance, view }: BalancedGroup): string {
+  const isSmall = balance === 'size' && view !== null && view.byCosts === undefined;
+  return isSmall ? 'buckets, until the replica sets hold a few MiB each' : balance;
 }
 
 function Preview({
