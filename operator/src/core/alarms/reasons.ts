@@ -168,7 +168,7 @@ export const EXPLAINED_REASONS = [
   {
     names: ['PodCrashing'],
     meaning:
-      'An instance has crashed. See the log of its previous run. The Cluster is `Stalled` from the third restart.',
+      'An instance has crashed. See the log of its previous run. The Cluster is `Stalled` from the third restart, until the pod clearly outlives its previous run.',
   },
   {
     names: ['PodRejected'],

@@ -79,7 +79,7 @@ const RULES: Disagreements<Observation> = {
     seen.isDegraded &&
     seen.isServed &&
     !seen.hasFault &&
-    !(seen.degradedReason === 'Flapping' && seen.calmMs < FLAPPING_MS),
+    !(isRecurring(seen) && seen.calmMs < FLAPPING_MS),
   'Degraded is not True, but a copy is missing': (seen) =>
     seen.missingCopies.length > 0 && !seen.hasRecovered && !seen.isDegraded && !seen.isChanging,
   'Degraded is not True, but etcd is down': (seen) =>
@@ -247,6 +247,12 @@ function locksOf(
 function isReachable({ world: { network }, kube }: Run, member: Member): boolean {
   const [own, other] = [member.container.host, kube.operator.host];
   return network.reaches(own, other) && network.reaches(other, own) && !hasSlowDisk(member);
+}
+
+/** A pod that has crashed again and again is reported until it has clearly outlived its previous run. */
+function isRecurring({ degradedReason, details }: Observation): boolean {
+  if (degradedReason === 'PodCrashing') return details.includes(' keeps crashing');
+  return degradedReason === 'Flapping';
 }
 
 function isWell({ isServed, hasFault, isDestinationDown, isChanging }: Observation): boolean {
