@@ -24,6 +24,8 @@ describe('what a caller with grants sees', () => {
     const full = sample(z.toJSONSchema(instanceStatusSchema, { io: 'input' })) as InstanceStatus;
     assert.deepEqual(JSON.stringify(statusWithoutQuotes(full)).match(/(?<=<)[\w.]+(?=>)/g), [
       '.rebalancers.reason',
+      '.rebalancers.cause',
+      '.rebalancers.byCosts.skews.message',
       '.archive.verdict.message',
       '.sealBreak.message',
       '.repair.reason',
