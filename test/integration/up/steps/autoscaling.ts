@@ -39,10 +39,16 @@ export function itAutoscales(up: OperatedCluster): void {
     return storages.map(([, count]) => count).join();
   }
 
+  /** The buckets are placed by size, so their counts are only about equal. */
+  async function areShared(): Promise<boolean> {
+    const [first = 0, second = 0, ...others] = (await buckets()).split(',').map(Number);
+    return first + second === 100 && Math.abs(first - second) <= 20 && others.length === 0;
+  }
+
   it('adds one replica set above the threshold, which then relieves the first', async () => {
     assert.equal(await buckets(), '100');
     assert.equal(await fillTo(450), undefined);
-    await up.wait('two storages share the buckets', async () => (await buckets()) === '50,50');
+    await up.wait('two storages share the buckets', areShared);
     await up.reaches('Realised');
     await up.reaches('Healthy', 'Degraded');
   });
@@ -51,6 +57,6 @@ export function itAutoscales(up: OperatedCluster): void {
     assert.match((await fillTo(2000)) ?? '', /MEMORY_FULL/);
     assert.equal((await up.request('GET', '/employee/e0')).status, 200);
     await up.reaches('AutoscalingLimitReached', 'Degraded');
-    assert.equal(await buckets(), '50,50');
+    assert.ok(await areShared(), await buckets());
   });
 }
