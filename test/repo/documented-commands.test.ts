@@ -190,6 +190,11 @@ const tested: readonly TestedCommand[] = [
     test: REBALANCE,
     words: ["tonearm(['plan', '--weight', 'set-2=2'])"],
   },
+  {
+    command: 'tonearm rebalance move --key acme --to employees-storage-2',
+    test: 'test/simulation/features/balance.test.ts',
+    words: ["rebalance('move', '--key', WHALE, '--to',"],
+  },
   { command: 'tonearm rebalance pause', test: REBALANCE, words: ["tonearm(['pause'])"] },
   { command: 'tonearm rebalance resume', test: REBALANCE, words: ["tonearm(['resume'])"] },
   {

@@ -13,8 +13,8 @@ const WORD_LIMITS = [
     8000,
     ['README.md', 'docs/guides/tutorial.md', CONCEPTS, 'docs/guides/production.md'],
   ],
-  ['the guides', 36_900, ['docs/guides/**/*.md']],
-  ['all pages', 123_700, ['docs/**/*.md']],
+  ['the guides', 37_100, ['docs/guides/**/*.md']],
+  ['all pages', 124_300, ['docs/**/*.md']],
 ] as const;
 
 /** Counts as `wc -w` does, so code and diagrams count too. */

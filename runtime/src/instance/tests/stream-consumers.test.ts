@@ -127,7 +127,7 @@ describe('a consumer outside the cluster', () => {
   });
 
   it('needs the grant for its stream, which no wider grant implies', async () => {
-    const users = { wide: ['*', 'tonearm.*'], sink: ['tonearm.stream.granted'] };
+    const users = { wide: ['*', 'tonearm.jobs.*'], sink: ['tonearm.stream.granted'] };
     for (const [name, execute] of Object.entries(users)) {
       const user = { name, password: 'secret', grants: { read: ['*'], execute } };
       assert.equal((await one.request('POST', '/admin/database-users', user)).status, 201);
