@@ -127,6 +127,8 @@ describe('a consumer outside the cluster', () => {
   });
 
   it('needs the grant for its stream, which no wider grant implies', async () => {
+    const widest = { name: 'widest', password: 'secret', grants: { execute: ['tonearm.*'] } };
+    assert.equal((await one.request('POST', '/admin/database-users', widest)).status, 400);
     const users = { wide: ['*', 'tonearm.jobs.*'], sink: ['tonearm.stream.granted'] };
     for (const [name, execute] of Object.entries(users)) {
       const user = { name, password: 'secret', grants: { read: ['*'], execute } };

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { rebalancerOverviewSchema } from '@tonearm/runtime/internal/contract';
 import type { Answer } from '../../../../runtime/src/testing/admin-request.ts';
 import type { OperatedCluster } from '../../../support/clusters/operated-cluster.ts';
 
@@ -50,6 +51,13 @@ export function itAutoscales(up: OperatedCluster): void {
     assert.equal(await fillTo(450), undefined);
     await up.wait('two storages share the buckets', areShared);
     await up.reaches('Realised');
+    await up.wait('each is within a twentieth of its share of the bytes', async () => {
+      const status = await up.tonearm('rebalance', 'status', '--output', 'json');
+      const { groups } = rebalancerOverviewSchema.parse(JSON.parse(status));
+      const { replicaSets } = groups.find(({ group }) => group === 'default')!;
+      const [first = 0, second = 0] = replicaSets.map(({ memoryBytes }) => memoryBytes ?? 0);
+      return Math.abs(first - second) < 0.05 * (first + second);
+    });
     await up.reaches('Healthy', 'Degraded');
   });
 
