@@ -103,6 +103,21 @@ describe('a replica set that has lost all its volumes', () => {
   });
 });
 
+describe('a new replica set', () => {
+  it('has lost no data while the others have committed its join, and its members have not', () => {
+    const snapshot = PODS.reduce(
+      (joining, pod) =>
+        editStatus(joining, pod, (status) => ({
+          ...status,
+          state: 'Unconfigured',
+          config: { ...status.config, version: 0 },
+        })),
+      observe(settledWorld()),
+    );
+    assert.deepEqual(tell(joinInstances(snapshot)), []);
+  });
+});
+
 describe('a member that has joined but never synced', () => {
   const empty = (snapshot: ClusterSnapshot, state: InstanceStateName = 'RolesConfigured') =>
     editStatus(snapshot, PODS[1]!, (status) => ({

@@ -46,11 +46,13 @@ export function isRestoreWanted(snapshot: ClusterSnapshot, replicaSet: ReplicaSe
 
 /**
  * Whether a replica set can be restored: the cluster has a backup destination, some member has restarted without
- * data, and no other member has any data.
+ * data, and no other member has any data. A blank instance that the config lists by its own UUID has lost nothing: it
+ * has yet to commit the change that joins it.
  */
 export function isRestorable(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const members = membersOf(snapshot, replicaSet);
-  if (!hasBackups(snapshot) || !members.some(isBlank)) return false;
+  const hasLoss = members.some((slot) => isBlank(slot) && !isPresent(slot));
+  if (!hasBackups(snapshot) || !hasLoss) return false;
   return members.every((slot) => isBlank(slot) || isEmptyMember(slot));
 }
 
