@@ -37,7 +37,7 @@ export class World<C extends OperatedCluster = OperatedCluster> {
   readonly agreement = new Agreement();
   /** Whether the current step has caused a shortage, which the status may report although clients are served. */
   hasFault = false;
-  /** Whether the rows are so uneven that the storages may have different bucket counts. */
+  /** Whether the run has given one key a large part of the data. */
   isSkewed = false;
   shape: Shape = FIRST_SHAPE;
   /** The manifest as it was before the current step. */
@@ -83,6 +83,11 @@ export class World<C extends OperatedCluster = OperatedCluster> {
 
   get manifest(): object {
     return manifestOf(this.shape, this.destination.path);
+  }
+
+  /** The rebalancer evens out sizes, and a cluster with more than a little data has a large key too (`ballast.ts`). */
+  get mayHaveUnevenCounts(): boolean {
+    return this.isSkewed || this.shape.data !== 'little';
   }
 
   count(name: string): void {

@@ -69,11 +69,11 @@ async function requireSpec({ cluster, workload }: World, shape: Shape): Promise<
   assert.deepEqual(setting, { value: shape.setting }, message);
 }
 
-async function requireBalance({ cluster, shape, isSkewed }: World): Promise<void> {
+async function requireBalance({ cluster, shape, mayHaveUnevenCounts }: World): Promise<void> {
   const counts = (await cluster.api.list<ReplicaSet>('replicasets'))
     .filter(({ metadata }) => metadata.name.includes('-storage-'))
     .map(({ status }) => status?.bucketCount);
-  if (isSkewed)
+  if (mayHaveUnevenCounts)
     assert.equal(
       counts.reduce((a = 0, b = Number.NaN) => a + b, 0),
       BUCKETS,

@@ -42,7 +42,7 @@ export const loseSet: Step = {
     const lost = await untilPasses(`the buckets of ${name}`, async () => {
       const map = bucketMapSchema.parse(await cluster.admin('GET', '/admin/rebalancer/map'));
       const buckets = bucketsOf(map, name);
-      assert.ok(world.isSkewed ? buckets.length > 0 : buckets.length === BUCKETS / shape.sets);
+      assert.ok(world.mayHaveUnevenCounts ? buckets.length > 0 : buckets.length === BUCKETS / shape.sets);
       return buckets;
     });
     await destroyVolumes(cluster, podsOf(shape, Number(set)));

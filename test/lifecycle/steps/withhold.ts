@@ -50,7 +50,8 @@ export const withhold: Step = {
         const counts = (await Promise.all([1, 2, 3].map(setOf))).map(
           ({ status }) => status?.bucketCount ?? 0,
         );
-        assert.deepEqual(counts, [BUCKETS / 2, BUCKETS / 2, 0], 'A single copy has got buckets.');
+        const [first = 0, second = 0, third] = counts;
+        assert.deepEqual([first + second, third], [BUCKETS, 0], 'A single copy has got buckets.');
       });
       await cluster.api.delete(`resourcequotas/${QUOTA}`);
       await awaitSettled(world, { ...shape, replicated: [...shape.replicated, 3] });
