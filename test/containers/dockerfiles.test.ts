@@ -11,6 +11,7 @@ import { run } from '../kubernetes/box/processes.ts';
 import { buildNodeBaseImage } from '../kubernetes/images/build-images.ts';
 import { npmSettings } from '../kubernetes/images/npm-settings.ts';
 import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
+import { onlyInSoak } from '../support/soak.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..');
 /** With these arguments of `setpriv`, a build ends when the test's process does. */
@@ -80,18 +81,23 @@ describe('the Dockerfiles', { skip, concurrency: 2 }, () => {
     await assertLean(image);
   });
 
-  it('build an application whose instance serves HTTP, without root and without build tools', async () => {
-    const image = await build('examples/employees/Dockerfile');
-    const script = `
+  // The Kubernetes tests build and run an application's image too, with `tonearm deploy`.
+  it(
+    'build an application whose instance serves HTTP, without root and without build tools',
+    onlyInSoak,
+    async () => {
+      const image = await build('examples/employees/Dockerfile');
+      const script = `
       TONEARM_INSTANCE_NAME=one TONEARM_WORKDIR=/dev/shm/instance TONEARM_CLUSTER_COOKIE=test-cookie "$@" >&2 &
       until wget -q -O /dev/null http://127.0.0.1:8081/health/live; do kill -0 $! || exit 1; sleep 0.5; done
       kill $!; wait $!; echo "served, exit $?"`;
-    assert.equal(
-      await image.run('sh', '-c', script, 'sh', ...image.entrypoint),
-      'served, exit 0\n',
-    );
-    await assertLean(image);
-  });
+      assert.equal(
+        await image.run('sh', '-c', script, 'sh', ...image.entrypoint),
+        'served, exit 0\n',
+      );
+      await assertLean(image);
+    },
+  );
 });
 
 interface Inspected {

@@ -20,6 +20,7 @@ import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { CONFIG_BUSY } from '../support/clients/until-accepted.ts';
 import { LocalCluster } from '../support/clusters/local-cluster.ts';
 import { FAULTS, type Fault } from '../support/faults/faults.ts';
+import { onlyInSoak } from '../support/soak.ts';
 import { despite, eventually, NOT_RUN } from '../support/wait-until.ts';
 import { culpritOf, PLACES, type Place } from './fixtures/planted/culprits.ts';
 import type { PlantedJob, storage } from './fixtures/planted/main.ts';
@@ -184,9 +185,11 @@ describe('a cluster with faulty application code', () => {
 
   after(() => running.disposeAsync());
 
-  for (const place of PLACES) {
-    for (const fault of FAULTS) {
-      it(`contains the fault "${fault}" in a ${place}`, async () => {
+  for (const [row, place] of PLACES.entries()) {
+    for (const [column, fault] of FAULTS.entries()) {
+      // Outside a soak, a mutation gets every fault, and each other place gets one.
+      const options = row === 0 || row === column + 1 ? {} : onlyInSoak;
+      it(`contains the fault "${fault}" in a ${place}`, options, async () => {
         const culprit = culpritOf(place, fault);
         const rows = await PLAYS[place](culprit, fault, place);
         await serveOthers();

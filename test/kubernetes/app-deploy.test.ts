@@ -1,5 +1,5 @@
 /**
- * Takes a created project to a serving cluster with its installed `tonearm deploy`, and then deploys two edits. This
+ * Takes a created project to a serving cluster with its installed `tonearm deploy`, and then deploys edits. This
  * file is the first of its lane, because it needs a Kubernetes without an operator.
  */
 import assert from 'node:assert/strict';
@@ -12,7 +12,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertPublishable, PACKAGES } from '../integration/journey/installation.ts';
 import { THIN_OUT } from '../support/projects/new-project.ts';
-import { isSoak } from '../support/soak.ts';
+import { isSoak, onlyInSoak } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { registryAddress } from './box/layout.ts';
 import { withKubernetes } from './cluster.ts';
@@ -213,7 +213,7 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.equal(await image(), deployed);
   });
 
-  it("fails with a broken role's error, while the old code keeps serving", async () => {
+  it("fails with a broken role's error, while the old code keeps serving", onlyInSoak, async () => {
     edit('roles/api.ts', 'Welcome', 'Goodbye');
     const init = "init() { throw new Error('the till is jammed'); },\n  functions:";
     edit('roles/storage.ts', 'functions:', init);

@@ -34,7 +34,7 @@ export const FEATURE_TESTS: FeatureTests = {
   'Faulty functions, overload, merges, a second site, hibernation, a frozen or lost replica set, and full storages':
     [
       'test/integration/lifecycle.test.ts',
-      'restores, merges, changes its site, hibernates, and keeps working when it is full',
+      'merges, changes its site, hibernates, and keeps working when it is full',
     ],
   'Live queries and access rules in browsers': [
     'test/integration/shop-page.test.ts',

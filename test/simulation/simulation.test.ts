@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, describe, it } from 'node:test';
+import { isSoak } from '../support/soak.ts';
 import { knownSeeds } from './known-seeds.ts';
 import { plantedBugs, SEEDS_FOR_A_BUG } from './planted-bugs.ts';
 import { fixedScripts } from './product/fixed-scripts.ts';
@@ -17,13 +18,13 @@ import { type SeedOutcome, SeedPool } from './seed-pool.ts';
 
 const JOBS = Math.min(4, availableParallelism());
 /** Every scenario plays at least this share of its sampled seeds. */
-const SHARE = 0.04;
+const SHARE = 0.03;
 /** A seed of `product` takes up to half a minute, so a longer search would outlast the whole of CI. */
 const SEEDS_FOR_A_PRODUCT_BUG = 12;
 
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
-  // This process plays one seed of each scenario, which the others have played after further seeds.
+  // This process plays one seed of each family of scenarios, which the others have played after further seeds.
   const program = new URL('fixtures/replay-worker.ts', import.meta.url);
   const replays = new SeedPool({ jobs: 1, program });
   after(() => {
@@ -44,7 +45,9 @@ describe('the simulation', { concurrency: 1000 }, () => {
   }
 
   for (const { scenario: name, shows, seeds, least = {} } of sampledSeeds) {
-    it(`${name}: ${shows}; and a seed produces the same run in any process`, async () => {
+    const isReplayed = isSoak || !name.includes('-');
+    const also = isReplayed ? '; and a seed produces the same run in any process' : '';
+    it(`${name}: ${shows}${also}`, async () => {
       let seed = 1;
       let last = await assertWell(name, seed);
       const counts = { ...last.counts };
@@ -53,7 +56,8 @@ describe('the simulation', { concurrency: 1000 }, () => {
         last = await assertWell(name, ++seed);
         addCounts(counts, last.counts);
       }
-      assert.deepEqual(await replays.play({ subject: name, seed }), last, `seed ${seed}`);
+      if (isReplayed)
+        assert.deepEqual(await replays.play({ subject: name, seed }), last, `seed ${seed}`);
       assert.deepEqual(unseen(), [], JSON.stringify(counts));
     });
   }

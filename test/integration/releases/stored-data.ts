@@ -100,8 +100,8 @@ export function testStateFolder(release: Release): void {
   });
 }
 
-/** A soak restores every stage, and other runs only `restored`. */
-export function testBackups(release: Release, restored: Stage): void {
+/** Every run verifies the archive and plans each restore. A soak restores every stage, and other runs only `restored`. */
+export function testBackups(release: Release, ...restored: readonly Stage[]): void {
   const application = path.join(root, release.application);
 
   it('passes verification, and has a restore plan for every stage', async (t) => {
@@ -119,7 +119,7 @@ export function testBackups(release: Release, restored: Stage): void {
     }
   });
 
-  for (const stage of isSoak ? STAGES : [restored]) {
+  for (const stage of isSoak ? STAGES : restored) {
     it(`is restored as it was after the stage "${stage}"`, async (t) => {
       const unpacked = unpackRelease(t, release, 'source');
       const { shop, recorded, backups, keyFiles } = unpacked;

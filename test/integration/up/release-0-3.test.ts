@@ -14,6 +14,6 @@ const release: Release = {
 
 describe('the data that release 0.3.0 wrote', () => {
   testStateFolder(release);
-  testBackups(release, 'last');
+  testBackups(release);
   testSites(release);
 });

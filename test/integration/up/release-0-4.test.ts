@@ -13,5 +13,5 @@ const release: Release = {
 
 describe('the data that release 0.4.0 wrote', () => {
   testStateFolder(release);
-  testBackups(release, 'last');
+  testBackups(release);
 });

@@ -1,6 +1,7 @@
 /**
  * Tests the last release's template and examples, unchanged, on the current runtime. Each passes its own tests. Each also
- * rolls from that release's runtime to the current one under writes, with its own manifest.
+ * rolls from that release's runtime to the current one under writes, with its own manifest. Only a soak rolls more than the
+ * shop.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -14,6 +15,7 @@ import type { shop as shopRole } from '../../../examples/shop/roles/shop.ts';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
 import { LONG_LEASE, Shop } from '../../local/fixtures/releases/shop.ts';
 import { extractPrograms, extractRuntime } from '../../support/released-runtime.ts';
+import { onlyInSoak } from '../../support/soak.ts';
 import { despite } from '../../support/wait-until.ts';
 import { LAST_RELEASE, needsLastRelease } from '../releases/last-release.ts';
 import { NEW_IMAGE, rollOutUnder } from '../releases/upgrade.ts';
@@ -115,7 +117,7 @@ describe(`the projects of ${LAST_RELEASE.name}`, needsLastRelease, () => {
       assert.match(stdout, /^# pass [1-9]\d*\n# fail 0\n# cancelled 0\n# skipped 0$/m);
     });
 
-    it(`rolls ${name} without losing a write`, async () => {
+    it(`rolls ${name} without losing a write`, name === 'shop' ? {} : onlyInSoak, async () => {
       await using cluster = new Shop(name);
       const images = { [NEW_IMAGE]: path.join(projects.current, name) };
       const memory = { formatVersion: 1, stateProvider: 'stateboard', images };

@@ -1,11 +1,11 @@
 /** Runs every row of `npm run bench` and its peer for a moment. Each row checks its own results, and no time is judged. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { parseArguments } from '../bench/arguments.ts';
-import { runFeatures } from '../bench/features/features.ts';
-import { table } from '../bench/features/table.ts';
-import { missingFor } from '../bench/install-missing.ts';
-import { Session } from '../bench/session.ts';
+import { parseArguments } from '../../bench/arguments.ts';
+import { runFeatures } from '../../bench/features/features.ts';
+import { table } from '../../bench/features/table.ts';
+import { missingFor } from '../../bench/install-missing.ts';
+import { Session } from '../../bench/session.ts';
 
 const missing = missingFor('features');
 const skip = missing.length > 0 && `no ${missing.join(', ')}`;
