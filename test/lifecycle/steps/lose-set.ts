@@ -42,7 +42,9 @@ export const loseSet: Step = {
     const lost = await untilPasses(`the buckets of ${name}`, async () => {
       const map = bucketMapSchema.parse(await cluster.admin('GET', '/admin/rebalancer/map'));
       const buckets = bucketsOf(map, name);
-      assert.ok(world.mayHaveUnevenCounts ? buckets.length > 0 : buckets.length === BUCKETS / shape.sets);
+      assert.ok(
+        world.mayHaveUnevenCounts ? buckets.length > 0 : buckets.length === BUCKETS / shape.sets,
+      );
       return buckets;
     });
     await destroyVolumes(cluster, podsOf(shape, Number(set)));
