@@ -13,7 +13,7 @@
  * bucket in a restore.
  */
 import { sameJson } from '../config/core/canonical-json.ts';
-import { enabledServers, topologyOf } from '../config/core/read-sections.ts';
+import { enabledServers, topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig, Server } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import type { Json } from '../contract/json.ts';
@@ -85,6 +85,8 @@ const RETRY_MS = 1000;
 const FAILURES_MAX = 30;
 /** During a snapshot, the leader is checked after the first time, and must respond before the second. */
 const LEADER_MS = { check: 30_000, max: 90_000 };
+/** How many cuts are discarded because a leader has yet to create its buckets. */
+const EARLY_CUTS_MAX = 30;
 
 export class BackupRun {
   readonly #cluster: Coordinator;
@@ -97,6 +99,7 @@ export class BackupRun {
   readonly #turns = new Map<string, number>();
   readonly #failures = new Map<string, number>();
   readonly #empty = new Set<string>();
+  #earlyCuts = 0;
 
   constructor(cluster: Coordinator, options: RunOptions) {
     this.#cluster = cluster;
@@ -174,6 +177,11 @@ export class BackupRun {
     const ends = await Promise.all(sets.map((set) => this.#try(set, () => this.#endOf(set))));
     const finishedMs = clock.wallMs();
     if (ends.includes(undefined)) return undefined;
+    const isEarly = sets.some((set, index) => this.#lacksBuckets(set, ends[index]));
+    if (isEarly && this.#earlyCuts++ < EARLY_CUTS_MAX) {
+      await clock.sleep(RETRY_MS, this.#options.signal);
+      return undefined;
+    }
     for (const [index, { uuid }] of sets.entries()) {
       Object.assign(this.#copies.get(uuid) ?? {}, {
         end: ends[index]?.end,
@@ -190,6 +198,15 @@ export class BackupRun {
     // end position that was chosen in this attempt, and the next attempt chooses new ones.
     this.#copies.clear();
     return undefined;
+  }
+
+  /** A leader creates its first buckets only after the config has assigned them. Until then they have no owner. */
+  #lacksBuckets({ uuid }: SavedSet, cut: Cut | undefined): boolean {
+    const assigned = Object.values(vshardGroupsOf(this.#cluster.config()))
+      .flatMap(({ assignment }) => assignment)
+      .filter((range) => range.replicaset_uuid === uuid)
+      .reduce((sum, { first, last }) => sum + last - first + 1, 0);
+    return (cut?.bucketRows ?? assigned) < assigned;
   }
 
   async #copyAll(): Promise<boolean> {

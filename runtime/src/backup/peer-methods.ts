@@ -46,6 +46,8 @@ const backupCutSchema = cutSchema.extend({
   disputed: disputedCopiesSchema.optional(),
   /** Whether the leader's config has encryption on. */
   isEncrypting: z.boolean(),
+  /** How many buckets the replica set has, or has had. The previous release does not report it. */
+  bucketRows: z.int().optional(),
 });
 
 export type Cut = z.infer<typeof backupCutSchema>;

@@ -4,6 +4,7 @@
  */
 
 import { type Position } from '../contract/instance-status.ts';
+import { bucketStatuses } from '../contract/sharding.ts';
 import type { TaskRegistry } from '../foundation/async/task-registry.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -84,12 +85,20 @@ export class SetCopier {
     const { storage } = this.#options;
     const { store } = storage.copies;
     await storage.read(() => undefined, { consistency: 'acknowledged' });
+    const { buckets } = store.usableEngine();
+    const bucketRows = bucketStatuses.reduce((sum, status) => sum + buckets.countOf(status), 0);
     const end = await store.drained();
     await this.#until('the followers', CUT_MS, () => storage.copies.inSyncEnd >= end.sequence);
     if (!storage.isWritable || !store.history.has(end)) throw new ClusterError('NO_LEADER');
     const disputed = this.#options.disputed();
     const isEncrypting = this.#options.stores.keys?.wanted !== undefined;
-    return { end, hasData: hasData(store), isEncrypting, ...(disputed && { disputed }) };
+    return {
+      end,
+      hasData: hasData(store),
+      isEncrypting,
+      bucketRows,
+      ...(disputed && { disputed }),
+    };
   }
 
   #poll(request: CopyRequest): CopyState {

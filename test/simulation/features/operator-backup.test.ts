@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { API_GROUP_VERSION as apiVersion, RESOURCES } from '@tonearm/operator/internal/api';
 import { backupOverviewSchema } from '@tonearm/runtime/internal/contract';
 import { defineRole } from '@tonearm/runtime/role';
+import { BucketService } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
 import { assertRestored } from '../../integration/up/steps/restored.ts';
 import { create } from '../../local/fixtures/backup/migration.ts';
 import { rows, spaces } from '../../local/fixtures/stored-formats/rows.ts';
@@ -45,7 +47,14 @@ describeSimulated('a cluster with a backup directory', () => {
     return source.wait('the archive', end, 500);
   }
 
-  it('takes scheduled and manual backups, and archives its WAL', async () => {
+  it('takes scheduled and manual backups, and archives its WAL', async (test) => {
+    // The automatic first backup begins as soon as the config assigns the buckets, and must wait for slow leaders.
+    const { createAssigned } = BucketService.prototype;
+    const slowly: typeof createAssigned = async function (this: BucketService, assignment) {
+      if (assignment.length > 0 && this.count === 0) await sleep(5000);
+      await createAssigned.call(this, assignment);
+    };
+    test.mock.method(BucketService.prototype, 'createAssigned', slowly);
     const spec = { clusterName: 'shop', schedule: '@yearly' };
     const schedule = { apiVersion, kind: 'ScheduledBackup', metadata: { name: 'yearly' }, spec };
     await source.launch(manifestOf('shop'));
@@ -76,6 +85,7 @@ describeSimulated('a cluster with a backup directory', () => {
       new RegExp(`${scheduled.status?.id} +shop +complete[^]*Recoverable: \\S+ to `),
     );
     await source.reaches('Archiving', 'WalArchived');
+    assert.equal(backupOverviewSchema.parse(await source.admin('backups')).failed, undefined);
     await client.close();
     await source.editSpec({ hibernate: true });
     await source.reaches('Hibernated', 'Hibernated');
