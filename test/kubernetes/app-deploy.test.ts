@@ -1,5 +1,5 @@
 /**
- * Takes a created project to a serving cluster with its installed `tonearm deploy`, and then deploys edits. This
+ * Takes a created project to a serving cluster with its installed `tonearm deploy`, and a soak then deploys edits. This
  * file is the first of its lane, because it needs a Kubernetes without an operator.
  */
 import assert from 'node:assert/strict';
@@ -172,24 +172,27 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.match(profile, /^\{"nodes":\[.*"samples":\[\d/);
   });
 
-  it('rolls out an edit with no failed write, and keeps the operator and a changed weight', async () => {
-    const patch = [{ op: 'replace', path: '/spec/replicaSets/1/weight', value: 2 }];
-    await kubectl('patch', 'tcl/shop', '--type=json', '-p', JSON.stringify(patch));
-    await kubectl('wait', 'tcl/shop', '--for=condition=UpToDate', '--timeout=120s');
-    const installed = await releases();
-    edit('roles/api.ts', 'Hello', 'Welcome');
-    const { code, output, errors } = await underWrites('edit', () => deploy('--yes', '-o', 'json'));
-    assert.equal(code, 0, errors);
-    assert.match(errors, /No declaration changes[^]*Keeping weight 2 for storage/);
-    assert.equal(await greeting(), 'Welcome world!');
-    const { image } = JSON.parse(output) as { readonly image: string };
-    const images = ['-l', 'tonearm.dev/replica-set', '-o=jsonpath={..spec.containers[0].image}'];
-    assert.deepEqual(
-      (await kubectl('get', 'pods', ...images)).split(' '),
-      Array(isSoak ? 6 : 4).fill(image),
-    );
-    assert.equal(await releases(), installed);
-  });
+  it(
+    'rolls out an edit with no failed write, and keeps the operator and a changed weight',
+    onlyInSoak,
+    async () => {
+      const patch = [{ op: 'replace', path: '/spec/replicaSets/1/weight', value: 2 }];
+      await kubectl('patch', 'tcl/shop', '--type=json', '-p', JSON.stringify(patch));
+      await kubectl('wait', 'tcl/shop', '--for=condition=UpToDate', '--timeout=120s');
+      const installed = await releases();
+      edit('roles/api.ts', 'Hello', 'Welcome');
+      const { code, output, errors } = await underWrites('edit', () =>
+        deploy('--yes', '-o', 'json'),
+      );
+      assert.equal(code, 0, errors);
+      assert.match(errors, /No declaration changes[^]*Keeping weight 2 for storage/);
+      assert.equal(await greeting(), 'Welcome world!');
+      const { image } = JSON.parse(output) as { readonly image: string };
+      const images = ['-l', 'tonearm.dev/replica-set', '-o=jsonpath={..spec.containers[0].image}'];
+      assert.deepEqual((await kubectl('get', 'pods', ...images)).split(' '), Array(6).fill(image));
+      assert.equal(await releases(), installed);
+    },
+  );
 
   it('points out a wrong namespace and a misspelled field before it builds', async () => {
     const elsewhere = await deploy('--dry-run', '--namespace=default');
@@ -202,7 +205,7 @@ describe('tonearm deploy in a created project', { skip }, () => {
     assert.match(errors, /is invalid: unknown field "spec\.failover\.fencing\.ttlSecnods"/);
   });
 
-  it('applies nothing if the check fails', async () => {
+  it('applies nothing if the check fails', onlyInSoak, async () => {
     edit('schema.ts', 'export const notes', 'throw new Error("a typo");\nexport const notes');
     const image = (): Promise<string> => kubectl('get', 'tcl/shop', '-o=jsonpath={.spec.image}');
     const deployed = await image();

@@ -69,36 +69,40 @@ describe('the size of a cluster on Kubernetes', () => {
     await writer.goesOn(kubernetes);
   });
 
-  it('grows again by a new instance on the retained PVC', async () => {
+  it('grows again by a new instance on the retained PVC', onlyInSoak, async () => {
     await employees.scale(set, 3);
     await employees.settled();
     assert.deepEqual(await membersOf(set), [`${set}-0`, `${set}-1`, third]);
     await writer.goesOn(kubernetes);
   });
 
-  it('shrinks when the instance to remove is the leader, after a switchover', async () => {
-    const { uuid } = await employees.status(third);
-    await kubernetes.waitUntil(
-      `${third} to be in sync`,
-      despite([...POD_DOWN, /has no leader/], async () => {
-        const leader = await employees.status(await employees.leaderOf(set));
-        return leader.replicaSet?.inSync.includes(uuid) === true;
-      }),
-    );
-    await employees.promote(third);
-    await kubernetes.waitUntil(
-      `${third} to lead`,
-      despite(
-        [UNANSWERED],
-        async () => (await employees.status(third)).replicaSet?.writable === true,
-      ),
-    );
-    await writer.goesOn(kubernetes);
-    await employees.scale(set, 2);
-    await employees.settled();
-    await goneFromKubernetes(third);
-    await writer.goesOn(kubernetes);
-  });
+  it(
+    'shrinks when the instance to remove is the leader, after a switchover',
+    onlyInSoak,
+    async () => {
+      const { uuid } = await employees.status(third);
+      await kubernetes.waitUntil(
+        `${third} to be in sync`,
+        despite([...POD_DOWN, /has no leader/], async () => {
+          const leader = await employees.status(await employees.leaderOf(set));
+          return leader.replicaSet?.inSync.includes(uuid) === true;
+        }),
+      );
+      await employees.promote(third);
+      await kubernetes.waitUntil(
+        `${third} to lead`,
+        despite(
+          [UNANSWERED],
+          async () => (await employees.status(third)).replicaSet?.writable === true,
+        ),
+      );
+      await writer.goesOn(kubernetes);
+      await employees.scale(set, 2);
+      await employees.settled();
+      await goneFromKubernetes(third);
+      await writer.goesOn(kubernetes);
+    },
+  );
 
   /**
    * Waits until the cluster is reconciled, and asserts the bucket count of each storage replica set. `expected` is

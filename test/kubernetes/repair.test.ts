@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { onlyInSoak } from '../support/soak.ts';
 import { despite, eventually } from '../support/wait-until.ts';
 import { withKubernetes } from './cluster.ts';
 import { Employees, productionManifest } from './fixtures/employees.ts';
@@ -80,30 +81,34 @@ describe('a cluster that loses copies', {
     });
   });
 
-  it('moves a volume off a drained node with the command that Degraded prints', async () => {
-    const follower = await employees.followerOf(SET);
-    const node = nodeOf(await employees.pod(follower));
-    await kubernetes.kubectl(['cordon', node]);
-    try {
-      await employees.kubectl('delete', 'pod', follower, '--wait=false');
-      const advice = /run (kubectl tonearm replace [^.]+)\./;
-      // The operator leaves the advice out while the leader's status is late.
-      const condition = await eventually(
-        'the advice',
-        async () => {
-          const found = await employees.condition('Degraded', 'True', 'PodUnschedulable');
-          assert.match(found.message, advice);
-          return found;
-        },
-        240_000,
-      );
-      assert.match(await obey(condition, advice), / replaced$/m);
-    } finally {
-      await kubernetes.kubectl(['uncordon', node]);
-    }
-    assert.notEqual(nodeOf(await employees.pod(follower)), node);
-    await redundant();
-  });
+  it(
+    'moves a volume off a drained node with the command that Degraded prints',
+    onlyInSoak,
+    async () => {
+      const follower = await employees.followerOf(SET);
+      const node = nodeOf(await employees.pod(follower));
+      await kubernetes.kubectl(['cordon', node]);
+      try {
+        await employees.kubectl('delete', 'pod', follower, '--wait=false');
+        const advice = /run (kubectl tonearm replace [^.]+)\./;
+        // The operator leaves the advice out while the leader's status is late.
+        const condition = await eventually(
+          'the advice',
+          async () => {
+            const found = await employees.condition('Degraded', 'True', 'PodUnschedulable');
+            assert.match(found.message, advice);
+            return found;
+          },
+          240_000,
+        );
+        assert.match(await obey(condition, advice), / replaced$/m);
+      } finally {
+        await kubernetes.kubectl(['uncordon', node]);
+      }
+      assert.notEqual(nodeOf(await employees.pod(follower)), node);
+      await redundant();
+    },
+  );
 
   it("replaces the volumes of the leader's deleted Node, and retains them", async () => {
     const survivor = await operatorNode(kubernetes);

@@ -5,8 +5,9 @@ import { howToReplay } from './scenario.ts';
 import { scenarios } from './scenarios.ts';
 import { SeedPool } from './seed-pool.ts';
 
-/** `simulation.test.ts` plays the earlier seeds of `product`. */
 const SEED = 3;
+/** A script that a seed draws takes too long for the quick tests. */
+const SCRIPTS: Readonly<Record<string, string>> = { product: 'sets=1 routers=1; crash-leader 3s' };
 
 describe('a few seeds of the simulation', () => {
   const pool = new SeedPool({ jobs: 1 });
@@ -14,8 +15,14 @@ describe('a few seeds of the simulation', () => {
 
   for (const scenario of scenarios.filter(({ name }) => !name.includes('-'))) {
     it(`finds no violation in seed ${SEED} of the scenario ${scenario.name}`, async () => {
-      const { violations } = await pool.play({ subject: scenario.name, seed: SEED });
-      assert.deepEqual(violations, [], `${violations.join('\n')}\n${howToReplay(scenario, SEED)}`);
+      const script = SCRIPTS[scenario.name];
+      const { violations } = await pool.play({ subject: scenario.name, seed: SEED, script });
+      const replay = howToReplay(
+        scenario,
+        SEED,
+        script === undefined ? {} : { script: `'${script}'` },
+      );
+      assert.deepEqual(violations, [], `${violations.join('\n')}\n${replay}`);
     });
   }
 });

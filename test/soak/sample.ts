@@ -1,7 +1,6 @@
 /** The soak suites that CI runs briefly, one for each kind of fault. The seeds are fixed, so only a change of code fails them. */
 export const SAMPLED_SUITES = [
   { name: 'chaos', seed: 1 },
-  { name: 'moving-buckets', seed: 2 },
   { name: 'stale-leader', seed: 3 },
   { name: 'disk-errors-set', seed: 4 },
   { name: 'crash-write', seed: 5 },

@@ -8,6 +8,7 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { THIN_OUT } from '../../support/projects/new-project.ts';
+import { onlyInSoak } from '../../support/soak.ts';
 import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { itIsInstalled, PACKAGES } from './installation.ts';
 import { openShopPage } from './shop-script.ts';
@@ -183,7 +184,7 @@ export function describeJourney(bin: string): void {
       assert.deepEqual(await host.stop(), [0, 0]);
     });
 
-    it('has test helpers that work under Vitest too', async () => {
+    it('has test helpers that work under Vitest too', onlyInSoak, async () => {
       mkdirSync(path.join(project, 'test/vitest'));
       for (const file of ['unit/shop', 'integration/failover']) {
         const text = tutorial.read(`test/${file}.spec.ts`).replace("'node:test'", "'vitest'");

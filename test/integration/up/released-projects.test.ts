@@ -1,7 +1,6 @@
 /**
- * Tests the last release's template and examples, unchanged, on the current runtime. Each passes its own tests. Each also
- * rolls from that release's runtime to the current one under writes, with its own manifest. Only a soak rolls more than the
- * shop.
+ * Tests the last release's template and examples, unchanged, on the current runtime. Each passes its own tests. In a soak, each
+ * also rolls from that release's runtime to the current one under writes, with its own manifest.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -117,7 +116,7 @@ describe(`the projects of ${LAST_RELEASE.name}`, needsLastRelease, () => {
       assert.match(stdout, /^# pass [1-9]\d*\n# fail 0\n# cancelled 0\n# skipped 0$/m);
     });
 
-    it(`rolls ${name} without losing a write`, name === 'shop' ? {} : onlyInSoak, async () => {
+    it(`rolls ${name} without losing a write`, onlyInSoak, async () => {
       await using cluster = new Shop(name);
       const images = { [NEW_IMAGE]: path.join(projects.current, name) };
       const memory = { formatVersion: 1, stateProvider: 'stateboard', images };
