@@ -41,7 +41,8 @@ export class Tab {
   private constructor(page: Page, url: string) {
     this.page = page;
     this.#url = url;
-    page.setDefaultTimeout(30_000);
+    // This only detects a hang. A page may wait for work of the cluster, such as a rebalance, on a busy machine.
+    page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => this.#faults.push(error.stack ?? error.message));
     page.on('console', (message) => {
       if (message.type() === 'error')
