@@ -8,9 +8,10 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { build } from 'rolldown';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { isSoak } from '../support/soak.ts';
 import { digestOf, type Found, playStep, type Row } from './fixtures/disk-restarts/steps.ts';
 
-const RESTARTS = 100;
+const RESTARTS = isSoak ? 100 : 30;
 const WRITER = path.join(import.meta.dirname, 'fixtures/disk-restarts/writer.ts');
 
 class Model {
@@ -54,7 +55,7 @@ async function runWriter(
 }
 
 describe('a disk space under inserts, updates and deletes', () => {
-  it('equals a model after each of 100 restarts, clean and killed, without a rebuild', async (test) => {
+  it('equals a model after each of many restarts, clean and killed, without a rebuild', async (test) => {
     const workdir = await mkdtemp(path.join(tmpdir(), 'tonearm-restarts-'));
     test.after(() => rm(workdir, { recursive: true }));
     // A bundle starts in a fraction of the time.
@@ -76,7 +77,7 @@ describe('a disk space under inserts, updates and deletes', () => {
       // The link keeps a new file from getting the same inode.
       if (round === 1) linkSync(file, link);
     }
-    assert.ok(model.after(acknowledged).count > 500);
+    assert.ok(model.after(acknowledged).count > 5 * RESTARTS);
     assert.equal(statSync(file).ino, statSync(link).ino);
   });
 });

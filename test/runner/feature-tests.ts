@@ -94,7 +94,7 @@ export const FEATURE_TESTS: FeatureTests = {
   ],
   'Restarts of disk spaces': [
     'test/local/disk-restarts.test.ts',
-    'equals a model after each of 100 restarts, clean and killed, without a rebuild',
+    'equals a model after each of many restarts, clean and killed, without a rebuild',
   ],
   'Indexes of disk spaces': [
     'test/integration/three-instances.test.ts',
