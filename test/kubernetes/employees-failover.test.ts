@@ -98,7 +98,7 @@ describe('the leader of a replica set on Kubernetes', () => {
     });
   });
 
-  it('is replaced while no operator is running', async () => {
+  it('is replaced while no operator is running', onlyInSoak, async () => {
     await scaleOperator(kubernetes, 0);
     const mend = (): Promise<void> => scaleOperator(kubernetes, 1);
     try {

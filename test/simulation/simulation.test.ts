@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, describe, it } from 'node:test';
-import { isSoak } from '../support/soak.ts';
+import { isSoak, onlyInSoak } from '../support/soak.ts';
 import { knownSeeds } from './known-seeds.ts';
 import { plantedBugs, SEEDS_FOR_A_BUG } from './planted-bugs.ts';
 import { fixedScripts } from './product/fixed-scripts.ts';
@@ -73,8 +73,8 @@ describe('the simulation', { concurrency: 1000 }, () => {
     });
   }
 
-  for (const { shows, script, seed = 1, counts = {}, reaches = [] } of fixedScripts) {
-    it(`the product ${shows}`, async () => {
+  for (const { shows, script, seed = 1, counts = {}, reaches = [], isVariant } of fixedScripts) {
+    it(`the product ${shows}`, isVariant === true ? onlyInSoak : {}, async () => {
       const outcome = await assertWell('product', seed, script);
       for (const [what, count] of Object.entries({ 'faults without a target': 0, ...counts }))
         assert.equal(outcome.counts[what] ?? 0, count, what);

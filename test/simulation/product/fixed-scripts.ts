@@ -1,6 +1,6 @@
 import type { Situation } from './situations.ts';
 
-/** The scripts that CI plays. Unlike a seed, a script keeps its meaning when a fault or a step is added. */
+/** The scripts that the tests play. Unlike a seed, a script keeps its meaning when a fault or a step is added. */
 export const fixedScripts: readonly {
   readonly shows: string;
   readonly script: string;
@@ -9,6 +9,8 @@ export const fixedScripts: readonly {
   /** Events that must occur exactly this often. */
   readonly counts?: Readonly<Record<string, number>>;
   readonly reaches?: readonly Situation[];
+  /** Whether only a soak plays it. */
+  readonly isVariant?: boolean;
 }[] = [
   {
     shows:
@@ -85,18 +87,21 @@ export const fixedScripts: readonly {
     script:
       'sets=2 replicas=1 routers=2 nodes=3; isolate-router 7.9s #335 +0.3s; crash-router 1.5s #172 +2.2s; delete-router 1.1s #456',
     seed: 25,
+    isVariant: true,
   },
   {
     shows: 'ends a backup whose replica set stays without a leader',
     script:
       'mode=stateful sets=2 replicas=2 routers=1 nodes=4; lose-last-in-sync-node 0.8s #906 +0.4s; config +0.3s; backup:keep-1 +0.7s; switchover 1.9s #372',
     seed: 200,
+    isVariant: true,
   },
   {
     shows: 'is not Ready while one router is on a stopped node and the other cannot join',
     script:
       'mode=stateful sets=2 replicas=2 routers=2 nodes=4; reboot-follower-node 33.1s #410 +0.1s; delete-router 1.3s #586',
     seed: 5396009,
+    isVariant: true,
   },
   {
     shows: 'archives during a tie between clocks, and says so after their correction',
@@ -110,6 +115,7 @@ export const fixedScripts: readonly {
       'mode=raft sets=1 replicas=3 nodes=5; ruin-follower-copy 1s +0s; mid-repair-lose-leader-volume 1s same @copy',
     seed: 2,
     counts: { 'printed commands': 2 },
+    isVariant: true,
   },
   {
     shows: "archives a restored router's WAL again after the loss of etcd",
