@@ -176,12 +176,7 @@ export class BackupRun {
       return undefined;
     const ends = await Promise.all(sets.map((set) => this.#try(set, () => this.#endOf(set))));
     const finishedMs = clock.wallMs();
-    if (ends.includes(undefined)) return undefined;
-    const isEarly = sets.some((set, index) => this.#lacksBuckets(set, ends[index]));
-    if (isEarly && this.#earlyCuts++ < EARLY_CUTS_MAX) {
-      await clock.sleep(RETRY_MS, this.#options.signal);
-      return undefined;
-    }
+    if (ends.includes(undefined) || (await this.#awaitsBuckets(sets, ends))) return undefined;
     for (const [index, { uuid }] of sets.entries()) {
       Object.assign(this.#copies.get(uuid) ?? {}, {
         end: ends[index]?.end,
@@ -200,7 +195,20 @@ export class BackupRun {
     return undefined;
   }
 
-  /** A leader creates its first buckets only after the config has assigned them. Until then they have no owner. */
+  /**
+   * A leader creates its first buckets only after the config has assigned them, and until then they have no owner. After a
+   * cut that is too early for them, this pauses and returns true.
+   */
+  async #awaitsBuckets(
+    sets: readonly SavedSet[],
+    ends: readonly (Cut | undefined)[],
+  ): Promise<boolean> {
+    const isEarly = sets.some((set, index) => this.#lacksBuckets(set, ends[index]));
+    if (!isEarly || this.#earlyCuts++ >= EARLY_CUTS_MAX) return false;
+    await this.#cluster.clock.sleep(RETRY_MS, this.#options.signal);
+    return true;
+  }
+
   #lacksBuckets({ uuid }: SavedSet, cut: Cut | undefined): boolean {
     const assigned = Object.values(vshardGroupsOf(this.#cluster.config()))
       .flatMap(({ assignment }) => assignment)

@@ -49,7 +49,7 @@ describeSimulated('a cluster with a backup directory', () => {
 
   it('takes scheduled and manual backups, and archives its WAL', async (test) => {
     // The automatic first backup begins as soon as the config assigns the buckets, and must wait for slow leaders.
-    const { createAssigned } = BucketService.prototype;
+    const createAssigned = Reflect.get(BucketService.prototype, 'createAssigned');
     const slowly: typeof createAssigned = async function (this: BucketService, assignment) {
       if (assignment.length > 0 && this.count === 0) await sleep(5000);
       await createAssigned.call(this, assignment);
