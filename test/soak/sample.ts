@@ -1,4 +1,4 @@
-/** The soak suites that CI runs briefly, one for each kind of fault. The seeds are fixed, so only a change of code fails them. */
+/** The soak suites that CI runs briefly. The seeds are fixed, so only a change of code fails them. */
 export const SAMPLED_SUITES = [
   { name: 'chaos', seed: 1 },
   { name: 'stale-leader', seed: 3 },
